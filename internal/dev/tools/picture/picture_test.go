@@ -68,6 +68,12 @@ func TestRead(t *testing.T) {
 	}
 }
 
+func TestReadLeavesOutProgressBar(t *testing.T) {
+	lines, err := read([]byte("a\r\n\rappend 10%\x1b[K\rappend 90%\x1b[K\r\x1b[Kb\r\n"), columns)
+	require.NoError(t, err)
+	require.Equal(t, []screenLine{{{style{}, 0, "a"}}, {{style{}, 0, "b"}}}, lines)
+}
+
 // FuzzRead checks that any accepted input can be rendered.
 func FuzzRead(f *testing.F) {
 	f.Add([]byte("\x1b[1;31mab\x1b[0m\r\n"))

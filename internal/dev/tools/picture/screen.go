@@ -39,8 +39,8 @@ type reader struct {
 	width  int
 }
 
-// read interprets text, newlines and styles for a terminal of the given width. It
-// rejects other control sequences, which would be drawn incorrectly.
+// read interprets text, newlines, styles and progress bars for a terminal of the given width.
+// It rejects other control sequences, which would be drawn incorrectly.
 func read(sent []byte, width int) ([]screenLine, error) {
 	r := &reader{width: width, lines: []screenLine{nil}}
 	for len(sent) > 0 {
@@ -57,8 +57,12 @@ func read(sent []byte, width int) ([]screenLine, error) {
 		case sent[0] == '\n':
 			r.newLine()
 			sent = sent[1:]
+		case bytes.HasPrefix(sent, []byte("\r\n")):
+			sent = sent[1:] // The line discipline sends a carriage return before each newline.
 		case sent[0] == '\r':
-			sent = sent[1:] // the line discipline sends one before each newline
+			// A progress bar appears only on a slow machine. It replaces its whole line, and erases it in the end.
+			r.lines[len(r.lines)-1], r.column = nil, 0
+			sent = sent[1:]
 		case sent[0] == '\t':
 			for n := 8 - r.column%8; n > 0; n-- {
 				r.letter(" ")
@@ -99,6 +103,9 @@ func (r *reader) letter(text string) {
 
 // escape interprets one control sequence.
 func (r *reader) escape(parameters string, final byte) error {
+	if final == 'K' && parameters == "" {
+		return nil // This erases the rest of the line, which is always empty.
+	}
 	if final != 'm' {
 		return fmt.Errorf("the control sequence %q%c cannot be drawn", parameters, final)
 	}
