@@ -91,7 +91,7 @@ func (m *cursorModel) cat(c catRun) {
 		require.Equal(m.t, exitOK, code)
 	}
 	if c.absent == "" && !m.mayWarn() {
-		require.Empty(m.t, stderr.String())
+		require.Empty(m.t, m.withoutDoubts(stderr.String()))
 	}
 	if c.limit > 0 {
 		require.LessOrEqual(m.t, out.lines, c.limit)
@@ -142,7 +142,23 @@ func (m *cursorModel) leftUnread(files []*modelFile) {
 		if f.saved < f.written || f.rest != "" {
 			m.unread = append(m.unread, f.path)
 		}
+		if l := f.log; l != nil && l.beginsAlike() && f.saved == 0 && f != l.current() {
+			l.inDoubt = true
+		}
 	}
+}
+
+// withoutDoubts removes the warnings that a log in doubt may have lost its oldest files.
+func (m *cursorModel) withoutDoubts(stderr string) (rest string) {
+	for line := range strings.Lines(stderr) {
+		isAbout := func(l *modelLog) bool {
+			return l.inDoubt && strings.HasPrefix(line, "jlq: "+m.abs(l.current().path)+": the file that was last read begins like")
+		}
+		if !slices.ContainsFunc(m.logs, isAbout) {
+			rest += line
+		}
+	}
+	return rest
 }
 
 // mayWarn reports whether a file is missing, or a line is unfinished.
@@ -158,7 +174,7 @@ func (m *cursorModel) caughtUp(files []*modelFile) {
 	for _, f := range files {
 		f.saved = f.written
 		if f.log != nil {
-			f.log.known = true
+			f.log.known, f.log.inDoubt = true, false
 			f.retired = f.written > 0 && f != f.log.current()
 		}
 	}

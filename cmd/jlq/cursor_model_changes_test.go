@@ -144,7 +144,7 @@ func (m *cursorModel) rotate(l *modelLog, midway func()) {
 			m.copyFile(f, to)
 			// If files begin alike, a reader could take the copy for an older file of which it has read nothing.
 			unread := slices.ContainsFunc(l.files, func(o *modelFile) bool { return o != f && o.saved == 0 })
-			if !unread || !l.padded && l.headers == 0 {
+			if !unread || !l.beginsAlike() {
 				midway()
 			}
 			m.note("truncate %s", f.path)

@@ -111,7 +111,13 @@ type modelLog struct {
 	late      []*modelFile // the files that are yet to arrive
 	// known means that a run has read the log. From then on, it must also find rotated files that its wildcard misses.
 	known bool
+	// inDoubt means that a run has stopped before a rotated file that begins like the later ones. If the file then loses
+	// its modification time, no reader can tell whether it remains, or has expired and left a later one as the oldest.
+	inDoubt bool
 }
+
+// beginsAlike reports whether the files of the log have the same first bytes.
+func (l *modelLog) beginsAlike() bool { return l.padded || l.headers > 0 }
 
 // modelFile is a sequence of lines, which keeps its identity when it is renamed, copied or compressed.
 type modelFile struct {

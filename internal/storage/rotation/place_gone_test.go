@@ -485,6 +485,28 @@ func TestHeaderDoesNotHideExpiredFiles(t *testing.T) {
 	})
 }
 
+// The cursor knows only the first bytes of unread files. Once a copy of the tree has changed their times, the same listing
+// results whether or not the oldest has expired. A false warning is better than a silent loss.
+func TestUnreadFilesThatBeginAlikeMayHaveExpired(t *testing.T) {
+	banner := strings.Repeat("-", MaxHeadBytes) + "\n"
+	for _, kept := range [][]string{{"a", "b"}, {"b", "c"}} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.deliver("app.log.0.gz", banner+"a\n")
+			c.deliver("app.log", banner+"b\n")
+			c.stops = true
+			require.Empty(t, c.quiet())
+
+			c.deliver("app.log.1.gz", banner+kept[0]+"\n")
+			c.deliver("app.log.0.gz", banner+kept[1]+"\n")
+			c.deliver("app.log", "")
+			require.Equal(t, kept, strings.Fields(strings.ReplaceAll(c.run(), "-", "")))
+			require.Len(t, c.warnings, 1)
+			require.Contains(t, c.warnings[0], "app.log: the file that was last read begins like")
+			require.Empty(t, c.quiet())
+		})
+	}
+}
+
 // The oldest file's name goes to one with only a header, which no place can claim. The other files show the shift.
 func TestShiftOfLowerNumbersShowsOldestFile(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {

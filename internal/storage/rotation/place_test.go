@@ -38,6 +38,7 @@ type placeClient struct {
 	access    sync.Mutex // held during each opening and read, because several goroutines order the files
 
 	skips    bool   // the next run skips all that is new, as -o end does
+	stops    bool   // the next run reads nothing, as when -n stops it in another log
 	restarts bool   // the client keeps its places in memory and goes on in a replaced file, as a follower without a cursor does
 	searches bool   // empty archives are not listed, as with --recursive
 	excluded string // a pattern for the names that are left out
@@ -110,6 +111,9 @@ func (c *placeClient) run() string {
 	places.ReportGaps(u)
 	var words []string
 	for _, p := range places.Unread(u) {
+		if c.stops {
+			break
+		}
 		if c.skips {
 			p.Skip()
 			continue
@@ -126,7 +130,7 @@ func (c *placeClient) run() string {
 		p.Close()
 		words = append(words, strings.Fields(string(text))...)
 	}
-	c.stored, c.skips = places.String(), false
+	c.stored, c.skips, c.stops = places.String(), false, false
 	return strings.Join(words, " ")
 }
 
