@@ -54,7 +54,8 @@ var positionHolders = []positionHolder{
 	}},
 	{name: "mirror-f", limits: mirrorLimits, start: keepsRunning("mirror -f LOG DIR/mirror"), poll: (*positionCell).readMirror},
 	{name: "page", limits: holderLimits{"rotate": harmful}, start: (*positionCell).serve, poll: (*positionCell).nextPage},
-	{name: "live-tail", except: "stopped", start: (*positionCell).serve, poll: (*positionCell).readEvents},
+	// The server's periodic measurement can find the copy before the tail does, and then tells the client to reconnect.
+	{name: "live-tail", except: "stopped", limits: holderLimits{"copy": harmful}, start: (*positionCell).serve, poll: (*positionCell).readEvents},
 	{name: "last-event-id", limits: holderLimits{"rotate": lossy}, start: (*positionCell).serve, poll: func(c *positionCell) {
 		c.readEvents()
 		c.disconnect()
