@@ -234,7 +234,25 @@ func lastOf(ops []porcupine.Operation, kind string) int {
 }
 
 func checkHistory(ops []porcupine.Operation) porcupine.CheckResult {
-	return porcupine.CheckOperationsTimeout(historyModel.ToModel(), ops, time.Minute)
+	return porcupine.CheckOperationsTimeout(historyModel.ToModel(), splitBatches(ops), time.Minute)
+}
+
+// splitBatches makes an operation of each record that an append has stored. These batches are not atomic, and a reader
+// does see a part of one whose index entries cross a page.
+func splitBatches(ops []porcupine.Operation) (split []porcupine.Operation) {
+	for _, op := range ops {
+		e := op.Output.(historyEvent)
+		if !strings.HasPrefix(e.Kind, "append") || e.Outcome != historyDone {
+			split = append(split, op)
+			continue
+		}
+		for i, value := range e.Values {
+			one := historyEvent{Kind: e.Kind, At: e.At + uint64(i), Values: []string{value}, Outcome: historyDone}
+			op.Input, op.Output = one, one
+			split = append(split, op)
+		}
+	}
+	return split
 }
 
 // historyModel is a list that only grows. Its state is the concatenation of the values, which all have the same length.
@@ -321,6 +339,8 @@ func TestHistoryModel(t *testing.T) {
 	}{
 		"in order":                     {porcupine.Ok, []op{{1, 2, done("append", 0, a)}, {3, 4, done("append", 1, b)}, {5, 6, done("scan", 0, a, b)}}},
 		"read before it is told":       {porcupine.Ok, []op{{1, 9, done("append", 0, a)}, {2, 3, done("get", 0, a)}}},
+		"read in part meanwhile":       {porcupine.Ok, []op{{1, 9, done("append", 0, a, b)}, {2, 3, done("scan", 0, a)}}},
+		"read in part afterward":       {porcupine.Illegal, []op{{1, 2, done("append", 0, a, b)}, {3, 4, done("scan", 0, a)}}},
 		"acknowledged and not seen":    {porcupine.Illegal, []op{{1, 2, done("append", 0, a)}, {3, 4, absent(0)}}},
 		"seen and gone":                {porcupine.Illegal, []op{{1, 9, done("append", 0, a)}, {2, 3, done("get", 0, a)}, {4, 5, absent(0)}}},
 		"lost":                         {porcupine.Illegal, []op{{1, 2, done("append", 0, a)}, {3, 4, done("append", 1, b)}, {5, 6, done("scan", 0, b)}}},
