@@ -173,6 +173,7 @@ func (o *Options) lockIndex(indexPath string, records vfs.Info) (vfs.Lock, error
 type noLock struct{}
 
 func (noLock) Info() vfs.Info { return vfs.Info{} }
+func (noLock) Claim()         {}
 func (noLock) Close() error   { return nil }
 
 // rebuildReason returns why the index cannot be extended, or "".

@@ -70,7 +70,7 @@ func (o *fileOwner) recover() (recovered, error) {
 // its signatures and an interrupted trim.
 func (o *fileOwner) recoverDir() (recovered, error) {
 	// Take the locks, and choose the segments to check.
-	if err := o.locks.Take(o.opts.FS, o.local.Path); err != nil {
+	if err := o.locks.TakeUnclaimed(o.opts.FS, o.local.Path); err != nil {
 		return recovered{}, err
 	}
 	meta, err := o.readMeta()
@@ -134,6 +134,7 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 	if err != nil {
 		return recovered{}, errors.Join(err, journal.Close())
 	}
+	o.locks.Claim()
 	o.postponed.set(postponed)
 	a.Prepare = o.postponed.run
 	if err := o.journal.settleAndClose(next); err != nil {

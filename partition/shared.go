@@ -31,8 +31,11 @@ func (o *fileOwner) lockShared(active *segment.Active) (taken hooks.Taken, err e
 	err = o.handoff.wait(o.releaseOnError(func() (err error) {
 		var ok bool
 		taken, ok, err = o.catchUp(active)
-		if err != nil || ok {
+		if err != nil {
 			return err
+		} else if ok {
+			o.locks.Claim()
+			return nil
 		}
 		if err := o.refuseEmptied(); err != nil {
 			return err
@@ -155,7 +158,7 @@ func (o *fileOwner) lockPlain(active *segment.Active) (ok bool, err error) {
 // that other writers have saved, and stores the durable watermark and the segment's creation time
 // in taken.
 func (o *fileOwner) lockDir(active *segment.Active, taken *hooks.Taken) (ok bool, err error) {
-	if err := o.locks.Take(o.opts.FS, o.local.Path); err != nil {
+	if err := o.locks.TakeUnclaimed(o.opts.FS, o.local.Path); err != nil {
 		return false, err
 	}
 	meta, exists, err := o.turnMeta.Read(o.opts.FS, o.local.Path)

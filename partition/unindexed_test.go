@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
@@ -97,6 +98,7 @@ func TestUnindexedOfRunningWriter(t *testing.T) {
 	require.Equal(t, want, read(t, early, 0))
 	lock, err := mem.Lock("/p")
 	require.NoError(t, err)
+	lock.Claim()
 	appendUnsynced(t, mem, "{}\n")
 	late := openReaderOn(t, &Options{FS: mem})
 	require.Equal(t, want[:2], read(t, late, 0))
@@ -129,6 +131,111 @@ func TestUnindexedBesideStartingWriter(t *testing.T) {
 	}
 }
 
+// A writer starts just before each file operation of a reader in turn, and pauses before each of its own changes in turn.
+// The reader must get every acknowledged record, wherever the recovery stands.
+func TestUnindexedDuringRecovery(t *testing.T) {
+	t.Parallel()
+	for _, crash := range []crashKind{indexBehind, indexEmpty, sharedWriterDied} {
+		for start, started := 0, true; started; start += testplan.Count(16, 8, 1) {
+			for pause, paused := 0, true; paused; pause++ {
+				started, paused = readDuringRecovery(t, crash, start, pause)
+			}
+		}
+	}
+}
+
+type crashKind string
+
+const (
+	indexBehind      crashKind = "the index is behind"
+	indexEmpty       crashKind = "the index is empty"   // recovery replaces it
+	sharedWriterDied crashKind = "a shared writer died" // another one is open, and recovers the log for its next append
+)
+
+// readDuringRecovery reports whether the reader has reached its operation start, and the writer its change pause.
+func readDuringRecovery(t *testing.T, crash crashKind, start, pause int) (started, paused bool) {
+	mem, want := crashedWithUnindexed(t, vfstest.DataLost)
+	if crash == indexEmpty {
+		saveInPlace(t, mem, unindexedFiles.Index, "")
+	}
+	shared := crash == sharedWriterDied
+	var left atomic.Int64 // the changes before the pause
+	left.Store(math.MaxInt64)
+	stopped, resume := make(chan bool, 2), make(chan struct{})
+	writerFS := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if (op.Kind.Changes() || op.Kind == vfstest.OpLock) && left.Add(-1) == -1 {
+			stopped <- true
+			<-resume
+		}
+		return nil
+	})
+	var w *Partition
+	recoverLog := func() (err error) {
+		w, err = Open("/p", &Options{FS: writerFS, Shared: shared})
+		return err
+	}
+	if shared {
+		require.NoError(t, recoverLog())
+		appendUnsynced(t, mem, "{}\n")
+		want = append(want, "{}")
+		recoverLog = func() error {
+			if _, conflict := errors.AsType[*ConflictError](w.AppendAt(0, line(0))); !conflict {
+				return errors.New("the append has no conflict")
+			}
+			return nil
+		}
+	}
+	appendUnsynced(t, mem, `{"torn":"tail`)
+	left.Store(int64(pause))
+
+	recovered := make(chan error, 1)
+	ops := 0
+	readerFS := vfstest.NewFault(mem, func(vfstest.Op) error {
+		if ops == start {
+			go func() {
+				recovered <- recoverLog()
+				stopped <- false
+			}()
+			started, paused = true, <-stopped
+		}
+		ops++
+		return nil
+	})
+	r, err := OpenReader("/p", &Options{FS: readerFS, Notify: func(n *reader.Notice) { t.Error(n) }})
+	require.NoError(t, err)
+	require.Equal(t, want, read(t, r, 0), "%s, operation %d, change %d", crash, start, pause)
+	require.NoError(t, r.Close())
+	close(resume)
+	if started {
+		require.NoError(t, <-recovered)
+	}
+	left.Store(math.MaxInt64)
+	if w != nil {
+		require.NoError(t, w.Close())
+	}
+	return started, paused
+}
+
+// A reader gets no line that a writer has yet to sync, even if that writer holds the lock for only one batch.
+func TestUnindexedOfUnfinishedAppend(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		mem, want := crashedWithUnindexed(t, vfstest.DataLost)
+		var appending atomic.Bool
+		var got []string
+		fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSync && op.Path == unindexedFiles.Records && appending.Swap(false) {
+				got = read(t, openReaderOn(t, &Options{FS: mem}), 0)
+			}
+			return nil
+		})
+		w := mustOpen(t, "/p", &Options{FS: fsys, Shared: shared})
+		appending.Store(true)
+		appendOne(t, w, 5)
+		require.NoError(t, w.Close())
+		require.Equal(t, want, got, "shared: %t", shared)
+	}
+}
+
 func TestUnindexedCannotBeSynced(t *testing.T) {
 	mem, want := crashedWithUnindexed(t, vfstest.DataLost)
 	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
@@ -144,6 +251,27 @@ func TestUnindexedCannotBeSynced(t *testing.T) {
 	require.Equal(t, notice.LinesUnindexed, notices[0].Code)
 	require.ErrorIs(t, notices[0], syscall.EIO)
 	require.Equal(t, 1, fsys.Syncs(), "a failed sync is not retried")
+}
+
+// The records file changes during each sync of a reader. The reader neither searches forever, nor retries a failed sync.
+func TestUnindexedKeepChanging(t *testing.T) {
+	for _, syncErr := range []error{nil, syscall.EIO} {
+		mem, _ := crashedWithUnindexed(t, vfstest.DataLost)
+		fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind != vfstest.OpSync {
+				return nil
+			}
+			saveInPlace(t, mem, unindexedFiles.Records, fileText(t, mem, unindexedFiles.Records))
+			return syncErr
+		})
+		_, next, err := openReaderOn(t, &Options{FS: fsys}).Log().Bounds(t.Context())
+		if syncErr == nil {
+			require.ErrorContains(t, err, "keep changing")
+		} else {
+			require.NoError(t, err)
+			require.EqualValues(t, 2, next)
+		}
+	}
 }
 
 // An inserted line pushes the last record beyond the index, and all entries still fit if the lines have equal lengths.

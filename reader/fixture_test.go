@@ -125,6 +125,7 @@ func (d disk) lock(t testing.TB) {
 	}
 	lock, err := d.fs.Lock(d.dir)
 	require.NoError(t, err)
+	lock.Claim()
 	t.Cleanup(func() { require.NoError(t, lock.Close()) })
 }
 

@@ -58,6 +58,8 @@ func (l *partitionSource) watermark() (start, next uint64, err error) {
 		if l.missingEnd != nil && isMissingSegment(err) {
 			l.missingEnd(err)
 			err = nil
+		} else if errors.Is(err, errIndexReplaced) {
+			more, err = true, nil
 		}
 		if err != nil || !more {
 			return ly.start, next, err

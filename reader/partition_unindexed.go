@@ -16,7 +16,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// This file lets reads reach the records that a crash has left after the end of the index, while no writer is running.
+// This file lets reads reach the records that a crash has left after the end of the index, until a writer has indexed them.
 
 // recountLast returns the number of records in seg, the last segment that has any. That includes those after the end
 // of its index which recovery would keep. size is the size that the caller has just found its records file to have, or
@@ -34,10 +34,32 @@ func (l *partitionSource) recountLast(seg *openSegment, size int64) (uint64, err
 			return n, err
 		}
 	}
-	if err := l.updateUnindexed(seg); err != nil {
-		return 0, err
+	for range maxSurveys {
+		if err := l.updateUnindexed(seg); err == nil {
+			return seg.recount()
+		} else if !errors.Is(err, segment.ErrStale) {
+			return 0, err
+		}
 	}
-	return seg.recount()
+	return 0, l.errFilesChanging()
+}
+
+// maxSurveys is far more than the number of searches that one recovery can interrupt.
+const maxSurveys = 100
+
+// errIndexReplaced reports that a recovery has rebuilt the index, so the segment must be opened again to find its end.
+var errIndexReplaced = errors.New("the index was replaced")
+
+// checkIndexName returns errIndexReplaced if the name of the index of seg refers to another file now.
+func (l *partitionSource) checkIndexName(seg *openSegment) error {
+	if l.pin != nil { // A pinned view keeps its files.
+		return nil
+	}
+	info, err := l.store.StatIndex(seg.Pair)
+	if err == nil && !info.Same(seg.IdxInfo) {
+		return errIndexReplaced
+	}
+	return ignoreMissing(err)
 }
 
 // updateUnindexed examines the lines after the index of seg, unless its files are unchanged since the last call.
@@ -58,10 +80,10 @@ func (l *partitionSource) updateUnindexed(seg *openSegment) error {
 	}
 	found, err := segment.FindUnindexed(l.opts.FS, seg.stored, listed, func() (segment.RecoverOptions, error) { return l.recoveryOptions(seg) })
 	if errors.Is(err, segment.ErrWriting) {
-		if old == nil {
-			return nil
+		if err := l.checkIndexName(seg); err != nil || old == nil {
+			return err
 		}
-		// Records that were read must not vanish while the new writer recovers the log.
+		// Records that were read must not vanish before the holder of the lock has indexed them.
 		var keep bool
 		if keep, err = old.Outstanding(seg.stored); keep {
 			return nil

@@ -1,7 +1,9 @@
 package vfs
 
-// showLock does nothing, because fcntl reports a flock on macOS.
-func showLock(*osFile, int16) {}
+// On macOS, fcntl reports a flock, and a record lock would conflict with it. Every holder therefore counts as claimed.
 
-// isLocked reports whether a process holds the flock of dir.
-func isLocked(dir *osFile) (bool, error) { return hasRecordLock(dir) }
+func showUnclaimed(*osFile) error { return nil }
+func showClaimed(*osFile)         {}
+func showNothing(*osFile)         {}
+
+func isClaimed(dir *osFile) (bool, error) { return hasRecordLock(dir, 0) }

@@ -1,11 +1,33 @@
 package vfs
 
 import (
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
+
+// A writer of 0.11.0 takes only the flock, and may be appending. Another writer's attempt to lock must not hide that.
+func TestBareFlockIsClaimed(t *testing.T) {
+	dir := t.TempDir()
+	f, err := os.Open(dir)
+	require.NoError(t, err)
+	defer f.Close()
+	require.NoError(t, unix.Flock(int(f.Fd()), unix.LOCK_EX))
+	info, err := OS.Stat(dir)
+	require.NoError(t, err)
+	if lockHolder(info) == 0 {
+		t.Skip("/proc/locks does not identify the files of this file system")
+	}
+	contender, err := osFS{}.wd.openExisting(dir, os.O_RDONLY)
+	require.NoError(t, err)
+	defer contender.Close()
+	require.ErrorIs(t, showUnclaimed(contender.(*osFile)), unix.EWOULDBLOCK)
+	claimed, err := OS.Claimed(dir)
+	require.NoError(t, err)
+	require.True(t, claimed)
+}
 
 func TestFlockHolder(t *testing.T) {
 	const table = `1: POSIX  ADVISORY  WRITE 11 08:02:131074 0 EOF
@@ -15,7 +37,8 @@ func TestFlockHolder(t *testing.T) {
 4: FLOCK  ADVISORY  WRITE 0 08:02:7 0 EOF
 5: FLOCK  ADVISORY  WRITE 55 fd:1a:7 0 EOF
 6: OFDLCK ADVISORY  WRITE -1 08:02:8 0 EOF
-7: FLOCK
+7: FLOCK  ADVISORY  READ 66 08:02:9 0 EOF
+8: FLOCK
 `
 	tests := []struct {
 		major, minor uint32
@@ -28,19 +51,23 @@ func TestFlockHolder(t *testing.T) {
 		{8, 2, 99, 0},     // waits only
 		{8, 2, 7, 0},      // outside of this process's view
 		{8, 2, 8, 0},
+		{8, 2, 9, 66}, // shared
 		{0xfd, 0x1a, 7, 55},
 		{8, 2, 13107, 0},
 	}
 	for _, tt := range tests {
 		info := Info{Dev: unix.Mkdev(tt.major, tt.minor), Ino: tt.ino}
-		require.Equal(t, tt.want, flockHolder([]byte(table), info), "%+v", tt)
+		pid, exclusive := flockHolder([]byte(table), info)
+		require.Equal(t, tt.want, pid, "%+v", tt)
+		require.Equal(t, pid != 0 && pid != 66, exclusive, "%+v", tt)
 	}
 }
 
 func FuzzFlockHolder(f *testing.F) {
 	f.Add([]byte("1: FLOCK  ADVISORY  WRITE 4711 08:02:131074 0 EOF\n"))
 	f.Fuzz(func(t *testing.T, table []byte) {
-		require.GreaterOrEqual(t, flockHolder(table, Info{Dev: unix.Mkdev(8, 2), Ino: 131074}), 0)
+		pid, _ := flockHolder(table, Info{Dev: unix.Mkdev(8, 2), Ino: 131074})
+		require.GreaterOrEqual(t, pid, 0)
 	})
 }
 

@@ -23,6 +23,9 @@ func (o osFS) Lock(name string) (Lock, error) {
 	}
 	f := file.(*osFile)
 	info, err := f.Stat()
+	if err == nil && info.Mode.IsDir() {
+		err = showUnclaimed(f)
+	}
 	if err == nil {
 		err = f.control("lock", func(fd int) error { return unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) })
 	}
@@ -33,36 +36,39 @@ func (o osFS) Lock(name string) (Lock, error) {
 		}
 		return nil, err
 	}
-	if info.Mode.IsDir() {
-		showLock(f, unix.F_RDLCK)
-	}
 	return &osLock{f, info}, nil
 }
 
-func (o osFS) Locked(dir string) (bool, error) {
+func (o osFS) Claimed(dir string) (bool, error) {
 	file, err := o.wd.openExisting(dir, os.O_RDONLY)
 	if err != nil {
 		return false, withOp(err, "test lock")
 	}
-	locked, err := isLocked(file.(*osFile))
-	return locked, errors.Join(err, file.Close())
+	claimed, err := isClaimed(file.(*osFile))
+	return claimed, errors.Join(err, file.Close())
 }
 
-// hasRecordLock reports whether fcntl finds a lock on any part of f.
-func hasRecordLock(f *osFile) (bool, error) {
-	lock := unix.Flock_t{Type: unix.F_WRLCK}
+// hasRecordLock reports whether fcntl finds a lock on f at or after the byte from.
+func hasRecordLock(f *osFile, from int64) (bool, error) {
+	lock := unix.Flock_t{Type: unix.F_WRLCK, Start: from}
 	err := f.control("test lock", func(fd int) error { return unix.FcntlFlock(uintptr(fd), unix.F_GETLK, &lock) })
 	return err == nil && lock.Type != unix.F_UNLCK, err
 }
 
 func (l *osLock) Info() Info { return l.info }
 
+func (l *osLock) Claim() {
+	if l.info.Mode.IsDir() {
+		showClaimed(l.f)
+	}
+}
+
 // Close unlocks explicitly. A forked child has a copy of every descriptor until it calls exec, and
 // that copy would keep the lock held.
 func (l *osLock) Close() error {
-	if l.info.Mode.IsDir() {
-		showLock(l.f, unix.F_UNLCK)
-	}
 	unlocked := l.f.control("unlock", func(fd int) error { return unix.Flock(fd, unix.LOCK_UN) })
+	if l.info.Mode.IsDir() {
+		showNothing(l.f)
+	}
 	return errors.Join(unlocked, l.f.Close())
 }

@@ -55,8 +55,8 @@ func (o osFS) Lock(name string) (Lock, error) {
 	return &osLock{f, info}, nil
 }
 
-// Locked reads the locked byte, which fails while another handle holds its lock.
-func (o osFS) Locked(dir string) (bool, error) {
+// Claimed reads the locked byte, which fails while another handle holds its lock.
+func (o osFS) Claimed(dir string) (bool, error) {
 	file, err := urlFS{osFS{wd: o.wd}}.Open(filepath.Join(dir, filename.DirLock), os.O_RDONLY, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
@@ -72,6 +72,9 @@ func (o osFS) Locked(dir string) (bool, error) {
 }
 
 func (l *osLock) Info() Info { return l.info }
+
+// Claim does nothing, because every holder counts as claimed.
+func (l *osLock) Claim() {}
 
 // Close unlocks explicitly, because Windows may delay the release of a closed handle's locks.
 func (l *osLock) Close() error {

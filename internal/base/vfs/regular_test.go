@@ -29,18 +29,21 @@ func TestOpenRegular(t *testing.T) {
 // TestLockRefusesAtOnce: who comes second does not wait.
 func TestLockRefusesAtOnce(t *testing.T) {
 	dir := t.TempDir()
-	lock, err := vfs.OS.Lock(dir)
-	require.NoError(t, err)
-	second := make(chan error, 1)
-	go func() {
-		_, err := vfs.OS.Lock(dir)
-		second <- err
-	}()
-	select {
-	case err := <-second:
-		require.ErrorIs(t, err, vfs.ErrLocked)
-	case <-time.After(5 * time.Second):
-		require.Fail(t, "it waits")
+	require.NoError(t, vfs.ReplaceFile(vfs.OS, dir+"/f", nil, 0o600))
+	for _, name := range []string{dir, dir + "/f"} {
+		lock, err := vfs.OS.Lock(name)
+		require.NoError(t, err)
+		second := make(chan error, 1)
+		go func() {
+			_, err := vfs.OS.Lock(name)
+			second <- err
+		}()
+		select {
+		case err := <-second:
+			require.ErrorIs(t, err, vfs.ErrLocked)
+		case <-time.After(5 * time.Second):
+			require.Fail(t, "it waits")
+		}
+		require.NoError(t, lock.Close())
 	}
-	require.NoError(t, lock.Close())
 }

@@ -56,9 +56,10 @@ type FS interface {
 	// the lock when the process exits.
 	Lock(name string) (Lock, error)
 
-	// Locked reports whether any process on this machine holds the lock of a directory. It takes no lock itself, so it
-	// cannot make a concurrent Lock fail.
-	Locked(dir string) (bool, error)
+	// Claimed reports whether any process on this machine holds the lock of a directory, and has called [Lock.Claim]. A
+	// holder that cannot show the difference counts too, such as any holder outside Linux, or a flock(1) that /proc/locks
+	// lists. Claimed takes no lock itself, so it cannot make a concurrent Lock fail.
+	Claimed(dir string) (bool, error)
 }
 
 // File is an open file. ReadAt, WriteAt and Sync are safe for concurrent use; the other methods are
@@ -130,6 +131,8 @@ func (i Info) Unchanged(j Info) bool {
 type Lock interface {
 	// Info describes the locked file, so that the caller can detect its replacement.
 	Info() Info
+	// Claim makes [FS.Claimed] report the lock of a directory, until Close. It does nothing for a file.
+	Claim()
 	// Close releases the lock.
 	Close() error
 }

@@ -124,7 +124,7 @@ func (c call) matters(mode string) bool {
 	case "write":
 		return mode == "always" || !strings.HasSuffix(c.file, ".index")
 	case "flock":
-		return c.nth == 1 // the second gives the lock up, which closing does too
+		return c.nth == 1 // a later one may give the lock up, which closing does too
 	case "pwrite64", "fdatasync", "fsync", "ftruncate", "renameat", "mkdirat":
 		return true
 	}

@@ -23,6 +23,16 @@ type heldLock struct {
 // Take adds a lock without waiting. It fails if name no longer refers to the locked file:
 // between the open and the lock, a directory can be renamed or a file replaced by an editor.
 func (l *Locks) Take(fsys vfs.FS, name string) error {
+	err := l.TakeUnclaimed(fsys, name)
+	if err == nil {
+		l.held[len(l.held)-1].lock.Claim()
+	}
+	return err
+}
+
+// TakeUnclaimed is like [Locks.Take] for the directory of a partition that may need recovery. Until [Locks.Claim], readers
+// still read the lines after the index that recovery keeps, so the caller must not append.
+func (l *Locks) TakeUnclaimed(fsys vfs.FS, name string) error {
 	lock, err := fsys.Lock(name)
 	if err != nil {
 		return err
@@ -36,6 +46,13 @@ func (l *Locks) Take(fsys vfs.FS, name string) error {
 	}
 	l.held = append(l.held, heldLock{name, lock})
 	return nil
+}
+
+// Claim tells readers to leave the lines after the index to the holder of the locks, which may roll them back.
+func (l *Locks) Claim() {
+	for _, h := range l.held {
+		h.lock.Claim()
+	}
 }
 
 // Holds reports whether info describes one of the locked files.

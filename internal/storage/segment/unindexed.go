@@ -19,8 +19,8 @@ import (
 )
 
 // A writer does not sync an index entry before it acknowledges the record, so a power loss can leave acknowledged records
-// after the end of the index. A kill or a copy of the files can leave lines there too. While no writer runs, a reader
-// finds the lines that the next recovery will keep, and holds their entries in memory. It writes nothing and takes no lock.
+// after the end of the index. A kill or a copy of the files can leave lines there too. Until a writer has recovered the
+// log, a reader finds the lines that recovery will keep, and holds their entries in memory. It writes nothing and takes no lock.
 //
 //	after the last index entry                  recovery               a reader
 //	valid lines                                 indexes them           syncs and reads them
@@ -29,17 +29,18 @@ import (
 //	a part of an atomic append                  drops it               reads none of it
 //	damage below the durable watermark          fails                  reports that it cannot read them
 //	valid lines, after a changed block          indexes them           reports that it cannot read them
-//	anything, while a writer holds the lock     does not run           reads none, because they may be rolled back
+//	anything, once a writer claims the lock     has ended              reads none, because they may be rolled back
 //
 // A reader takes these steps:
 //
 //	step                          what it guards against
 //	note the state of the files
-//	test the writer's lock        lines that a running writer has yet to acknowledge or roll back
+//	test the writer's claim       lines that a running writer has yet to acknowledge or roll back
 //	survey the lines              those that recovery would drop
 //	check the last indexed block  old records that an inserted line has pushed beyond the index
 //	sync the records              a power loss that removes records after they were read, so that their offsets are reused
 //	compare the state             a writer that has started meanwhile, and has put new lines in place of a torn tail
+//	start again after a change    a recovery that has changed the files, but has yet to index the lines
 //
 // A crash of the reader at any step changes nothing, except that the lines may have become durable.
 
@@ -56,12 +57,15 @@ type Unindexed struct {
 // ErrWriting reports that a writer is at work, so the lines after the index are its to publish.
 var ErrWriting = errors.New("a writer is running")
 
+// ErrStale reports that the files have changed during a search, as in a recovery, so the caller must search again.
+var ErrStale = errors.New("the files have changed")
+
 // FindUnindexed returns the entries of the lines that recovery would keep after the first listed records of h. h is
 // the last segment of a partition, and its Idx must be the index file itself. load returns the options of that
 // recovery; only those that decide which lines stay are used. The result is nil if the index covers the file.
 //
-// A failure is stored in the result, because a failed sync must not be retried. The error is [ErrWriting], or one that
-// may pass, such as a lack of file descriptors.
+// A failure is stored in the result, because a failed sync must not be retried. The error is [ErrWriting], [ErrStale], or
+// one that may pass, such as a lack of file descriptors.
 func FindUnindexed(fsys vfs.FS, h *Handle, listed uint64, load func() (RecoverOptions, error)) (*Unindexed, error) {
 	u := new(Unindexed)
 	var err error
@@ -72,8 +76,8 @@ func FindUnindexed(fsys vfs.FS, h *Handle, listed uint64, load func() (RecoverOp
 	if end, err := index.Entry(h.Idx, index.Count(u.idx.Size)); err == nil && end == u.rec.Size {
 		return nil, nil // An entry beyond the file may be garbage, so it is left to the survey.
 	}
-	locked, err := fsys.Locked(filepath.Dir(h.Records))
-	if locked {
+	claimed, err := fsys.Claimed(filepath.Dir(h.Records))
+	if claimed {
 		return nil, ErrWriting
 	}
 	// A shared writer may have just indexed the lines and released its lock. That is common, and the survey is costly.
@@ -90,8 +94,10 @@ func FindUnindexed(fsys vfs.FS, h *Handle, listed uint64, load func() (RecoverOp
 	if err == nil && len(u.entries) > 0 {
 		err = u.checkLastBlock(fsys, h, listed)
 	}
+	syncFailed := false
 	if err == nil && len(u.entries) > 0 {
 		err = syncForReader(fsys, h)
+		syncFailed = err != nil
 	}
 	if vfs.Exhausted(err) || errors.Is(err, ErrWriting) || errors.Is(err, fs.ErrClosed) {
 		return nil, err
@@ -99,19 +105,23 @@ func FindUnindexed(fsys vfs.FS, h *Handle, listed uint64, load func() (RecoverOp
 	if err != nil {
 		u.Err, u.entries = err, nil
 	}
-	if changed := u.confirm(h); changed != nil {
+	if changed := u.confirm(h); changed != nil && !syncFailed {
 		return nil, changed
 	}
 	return u, nil
 }
 
-// confirm returns [ErrWriting] if the files of h have changed since u noted their state.
+// confirm returns [ErrStale] if the files of h have changed since u noted their state. It returns [ErrWriting] if the
+// records have grown, which no recovery causes.
 func (u *Unindexed) confirm(h *Handle) error {
-	current, err := u.Describes(h)
-	if err == nil && !current {
+	rec, idx, err := statBoth(h)
+	switch {
+	case err != nil || rec.Unchanged(u.rec) && idx.Unchanged(u.idx):
+		return err
+	case rec.Size > u.rec.Size:
 		return ErrWriting
 	}
-	return err
+	return ErrStale
 }
 
 func statBoth(h *Handle) (rec, idx vfs.Info, err error) {

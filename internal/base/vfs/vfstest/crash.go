@@ -194,7 +194,7 @@ func (c change) sectors(yield func(change) bool) {
 // clone copies the durable state and the pending changes.
 func (m *Mem) clone() *Mem {
 	copies := map[*node]*node{}
-	c := &Mem{root: m.root.clone(copies), last: m.last, locks: map[*node]bool{}}
+	c := &Mem{root: m.root.clone(copies), last: m.last, locks: map[*node]*memLock{}}
 	for _, old := range m.names {
 		change := slices.Clone(old)
 		for i, e := range change {

@@ -184,9 +184,9 @@ func (f *Fault) Stat(name string) (vfs.Info, error) {
 	return get(f, Op{Kind: OpStat, Path: name}, func() (vfs.Info, error) { return f.fs.Stat(name) })
 }
 
-// Locked implements [vfs.FS]. It counts as an [OpStat].
-func (f *Fault) Locked(dir string) (bool, error) {
-	return get(f, Op{Kind: OpStat, Path: dir}, func() (bool, error) { return f.fs.Locked(dir) })
+// Claimed implements [vfs.FS]. It counts as an [OpStat].
+func (f *Fault) Claimed(dir string) (bool, error) {
+	return get(f, Op{Kind: OpStat, Path: dir}, func() (bool, error) { return f.fs.Claimed(dir) })
 }
 
 // Lstat implements [vfs.FS].

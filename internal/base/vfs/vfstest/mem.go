@@ -28,7 +28,7 @@ type Mem struct {
 	root  *node
 	last  uint64       // the last inode number assigned
 	names []nameChange // the directory changes that are not yet synced, in order
-	locks map[*node]bool
+	locks map[*node]*memLock
 	dead  bool // the file system has crashed
 }
 
@@ -64,7 +64,7 @@ type entry struct {
 
 // NewMem returns an empty file system.
 func NewMem() *Mem {
-	m := &Mem{locks: map[*node]bool{}}
+	m := &Mem{locks: map[*node]*memLock{}}
 	m.root = m.newNode(fs.ModeDir | 0o700)
 	return m
 }

@@ -3,6 +3,7 @@ package vfstest
 import (
 	"io/fs"
 	"os"
+	"sync/atomic"
 
 	"example.com/jlq/internal/base/vfs"
 )
@@ -15,9 +16,9 @@ func (m *Mem) Lock(name string) (l vfs.Lock, err error) {
 		if err != nil {
 			return err
 		}
-		if busy = m.locks[n]; !busy {
-			m.locks[n] = true
-			l = &memLock{m: m, node: n, name: name, info: n.info()}
+		if busy = m.locks[n] != nil; !busy {
+			m.locks[n] = &memLock{m: m, node: n, name: name, info: n.info()}
+			l = m.locks[n]
 		}
 		return nil
 	})
@@ -27,14 +28,14 @@ func (m *Mem) Lock(name string) (l vfs.Lock, err error) {
 	return l, err
 }
 
-// Locked implements [vfs.FS].
-func (m *Mem) Locked(dir string) (locked bool, err error) {
+// Claimed implements [vfs.FS].
+func (m *Mem) Claimed(dir string) (claimed bool, err error) {
 	err = m.do("test lock", dir, func() error {
 		n, err := m.find(dir)
-		locked = m.locks[n]
+		claimed = m.locks[n] != nil && m.locks[n].claimed.Load()
 		return err
 	})
-	return locked, err
+	return claimed, err
 }
 
 // memLock locks a node, not a name.
@@ -44,9 +45,13 @@ type memLock struct {
 	name   string
 	info   vfs.Info
 	closed bool
+
+	claimed atomic.Bool
 }
 
 func (l *memLock) Info() vfs.Info { return l.info }
+
+func (l *memLock) Claim() { l.claimed.Store(true) }
 
 func (l *memLock) Close() error {
 	return l.m.do("unlock", l.name, func() error {
