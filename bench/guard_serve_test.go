@@ -62,8 +62,8 @@ func TestSharedAppendDoesNotGrow(t *testing.T) {
 
 // requestLimits are the system calls on files that a request may make. They may fall, but not rise.
 var requestLimits = map[string]int{
-	"partition get": 11, "partition page": 54, "partition append": 33, "partition fetch": 13, "partition ack": 17,
-	"topic get": 16, "topic page": 82, "topic append": 45, "topic fetch": 12, "topic ack": 16,
+	"partition get": 11, "partition page": 54, "partition append": 31, "partition fetch": 13, "partition ack": 17,
+	"topic get": 16, "topic page": 82, "topic append": 43, "topic fetch": 12, "topic ack": 16,
 }
 
 // The system calls of a request do not depend on the number of segments, groups and dead letters.

@@ -22,8 +22,8 @@ func (o osFS) Lock(name string) (Lock, error) {
 		return nil, withOp(err, "lock")
 	}
 	f := file.(*osFile)
-	info, err := f.Stat()
-	if err == nil && info.Mode.IsDir() {
+	info := f.opened
+	if info.Mode.IsDir() {
 		err = showUnclaimed(f)
 	}
 	if err == nil {
