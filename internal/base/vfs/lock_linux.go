@@ -42,10 +42,11 @@ func setRecordLock(dir *osFile, kind int16, n int64) error {
 
 // isClaimed also consults /proc/locks, because a holder need not set a record lock: it may be flock(1) or an earlier release.
 func isClaimed(dir *osFile) (bool, error) {
-	if shown, err := hasRecordLock(dir, 0); err != nil {
+	if claimed, err := hasRecordLock(dir, unclaimedBytes); claimed || err != nil {
+		return claimed, err
+	}
+	if shown, err := hasRecordLock(dir, 0); shown || err != nil {
 		return false, err
-	} else if shown {
-		return hasRecordLock(dir, unclaimedBytes)
 	}
 	info, err := dir.Stat()
 	if err != nil {
@@ -54,7 +55,7 @@ func isClaimed(dir *osFile) (bool, error) {
 	if _, exclusive := flockHolder(lockTable(), info); !exclusive {
 		return false, nil
 	}
-	// The holder may have taken both locks since the first test.
+	// The holder may have taken both locks since those tests.
 	shown, err := hasRecordLock(dir, 0)
 	return err == nil && !shown, err
 }
