@@ -116,12 +116,17 @@ func FindUnindexed(fsys vfs.FS, h *Handle, listed uint64, load func() (RecoverOp
 func (u *Unindexed) confirm(h *Handle) error {
 	rec, idx, err := statBoth(h)
 	switch {
-	case err != nil || rec.Unchanged(u.rec) && idx.Unchanged(u.idx):
+	case err != nil || u.noted(rec, idx):
 		return err
 	case rec.Size > u.rec.Size:
 		return ErrWriting
 	}
 	return ErrStale
+}
+
+// noted reports whether rec and idx are the state of the files that u has noted.
+func (u *Unindexed) noted(rec, idx vfs.Info) bool {
+	return rec.Unchanged(u.rec) && idx.Unchanged(u.idx)
 }
 
 func statBoth(h *Handle) (rec, idx vfs.Info, err error) {
@@ -209,7 +214,7 @@ func syncForReader(fsys vfs.FS, h *Handle) error {
 // Describes reports whether the files of h are as they were when u was made. The Idx of h must be the index file itself.
 func (u *Unindexed) Describes(h *Handle) (bool, error) {
 	rec, idx, err := statBoth(h)
-	return err == nil && rec.Unchanged(u.rec) && idx.Unchanged(u.idx), err
+	return err == nil && u.noted(rec, idx), err
 }
 
 // Outstanding reports whether the index file of h still lacks some of the entries of u.
