@@ -54,8 +54,7 @@ var positionHolders = []positionHolder{
 	}},
 	{name: "mirror-f", limits: mirrorLimits, start: keepsRunning("mirror -f LOG DIR/mirror"), poll: (*positionCell).readMirror},
 	{name: "page", limits: holderLimits{"rotate": harmful}, start: (*positionCell).serve, poll: (*positionCell).nextPage},
-	// The server's periodic measurement can find the copy before the tail does, and then tells the client to reconnect.
-	{name: "live-tail", except: "stopped", limits: holderLimits{"copy": harmful}, start: (*positionCell).serve, poll: (*positionCell).readEvents},
+	{name: "live-tail", except: "stopped", start: (*positionCell).serve, poll: (*positionCell).readEvents},
 	{name: "last-event-id", limits: holderLimits{"rotate": lossy}, start: (*positionCell).serve, poll: func(c *positionCell) {
 		c.readEvents()
 		c.disconnect()
@@ -390,6 +389,10 @@ func (c *positionCell) readEvents() {
 			c.saved = value
 		case field == "event":
 			event = value
+		case field == "data" && event == "error" && c.event.name == "copy" && strings.Contains(value, "reconnect with the last ID"):
+			// The server's periodic measurement has found the copy before the tail did. The next poll follows its advice.
+			c.disconnect()
+			return
 		case field == "data" && (event == "warning" || event == "error"):
 			fmt.Fprintln(&c.report, value)
 		case field == "data":
