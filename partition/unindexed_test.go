@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -257,11 +258,16 @@ func TestUnindexedCannotBeSynced(t *testing.T) {
 func TestUnindexedKeepChanging(t *testing.T) {
 	for _, syncErr := range []error{nil, syscall.EIO} {
 		mem, _ := crashedWithUnindexed(t, vfstest.DataLost)
+		changed := time.Now()
 		fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if op.Kind != vfstest.OpSync {
 				return nil
 			}
-			saveInPlace(t, mem, unindexedFiles.Records, fileText(t, mem, unindexedFiles.Records))
+			// The time is set, because the clock of Windows may not advance between two writes.
+			changed = changed.Add(time.Second)
+			f, err := mem.Open(unindexedFiles.Records, os.O_RDWR, 0)
+			require.NoError(t, err)
+			require.NoError(t, errors.Join(f.SyncModTime(changed), f.Close()))
 			return syncErr
 		})
 		_, next, err := openReaderOn(t, &Options{FS: fsys}).Log().Bounds(t.Context())
