@@ -221,7 +221,9 @@ func (m *cursorModel) replaceAndCat() {
 func (m *cursorModel) passesForRotated(f *modelFile) bool {
 	name := strings.TrimSuffix(filepath.Base(f.path), filepath.Ext(f.path))
 	hasName := func(o *modelFile) bool { return filepath.Base(o.path) == name }
-	return !slices.ContainsFunc(f.log.files, hasName) && slices.ContainsFunc(m.logs, func(l *modelLog) bool { return hasName(l.current()) })
+	// The other app.log need not be a current file, because winston goes on from it to app1.log.
+	holdsName := func(l *modelLog) bool { return slices.ContainsFunc(l.files, hasName) }
+	return !holdsName(f.log) && slices.ContainsFunc(m.logs, holdsName)
 }
 
 // cutOutput is a stdout that fails once it has accepted some bytes.

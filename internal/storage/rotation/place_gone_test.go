@@ -172,6 +172,30 @@ func TestOldDirOfOneOfTwoLogsStopsNoJob(t *testing.T) {
 	})
 }
 
+// One program goes on from app.log.3 to app.log.4, and another from app.log to app1.log. While only the second has an
+// app.log, the names are those of an olddir, where a new app.log.4 is routine. Its lines must come in any case.
+func TestOverwrittenFileIsReportedUnlessItSeemsRotated(t *testing.T) {
+	for first, warns := range map[string]bool{"app.log": false, "app0.log": true} {
+		t.Run(first, func(t *testing.T) {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				c.deliver("a/app.log.3", "a\n")
+				c.deliver("b/"+first, "b\n")
+				c.run()
+				c.deliver("a/app.log.4", "c\n")
+				c.deliver("b/app1.log", "d\n")
+				require.ElementsMatch(t, []string{"c", "d"}, strings.Fields(c.quiet()))
+
+				c.deliver("a/app.log.4", "e\n")
+				c.add(filepath.FromSlash("b/app1.log"), "f\n")
+				require.ElementsMatch(t, []string{"e", "f"}, strings.Fields(c.run()))
+				require.Empty(t, c.failures)
+				require.Equal(t, warns, len(c.warnings) > 0, c.warnings)
+				require.Empty(t, c.quiet())
+			})
+		})
+	}
+}
+
 func TestRotatedFilesGetNameOfMissingLog(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
 		c.add("app.log", "a\n")
