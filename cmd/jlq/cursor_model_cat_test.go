@@ -78,7 +78,7 @@ func (m *cursorModel) cat(c catRun) {
 		out.killed()
 		m.leftUnread(present)
 		return
-	case len(present) == 0:
+	case !slices.ContainsFunc(present, (*modelFile).exists):
 		require.Equal(m.t, exitUsage, code)
 		return
 	case reportsUnread && m.selection == "several" && strings.Contains(stderr.String(), "no such log"):

@@ -134,6 +134,9 @@ type modelFile struct {
 	retired bool   // a run has read the file since its rotation, so deleting it does not look like a replacement
 }
 
+// exists is false for a file that was deleted, or is yet to arrive.
+func (f *modelFile) exists() bool { return f.log == nil || slices.Contains(f.log.files, f) }
+
 const modelHeader = `{"level":"info","msg":"log opened"}` + "\n"
 
 func newCursorModel(t *testing.T, scheme int, oneSet bool) *cursorModel {

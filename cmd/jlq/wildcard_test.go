@@ -106,6 +106,26 @@ func TestCursorWithoutCurrentFile(t *testing.T) {
 	}
 }
 
+// Retention has emptied the directory of the old files, and that of the log is missing for one run.
+func TestCursorOutlastsSearchWithoutLogs(t *testing.T) {
+	const job = "cat --cursor-file @cursor --recursive @logs"
+	record := func(n int) string { return fmt.Sprintf(`{"ts":%d,"level":"info","msg":"m"}`, 1772441400+n) }
+	d := logFolder{t, t.TempDir()}
+	live, old := filepath.Join(d.dir, "logs", "live"), filepath.Join(d.dir, "logs", "old")
+	require.NoError(t, os.MkdirAll(live, 0o700))
+	require.NoError(t, os.MkdirAll(old, 0o700))
+	d.add("logs/old/app.log.1", record(1))
+	d.add("logs/live/app.log", record(2))
+	d.prints(job, record(2)+" "+record(1)) // A search reads directories in the order of their paths.
+
+	d.add("logs/live/app.log", record(3))
+	require.NoError(t, os.Remove(filepath.Join(old, "app.log.1")))
+	require.NoError(t, os.Rename(live, filepath.Join(d.dir, "absent")))
+	d.fails(job, "found no logs")
+	require.NoError(t, os.Rename(filepath.Join(d.dir, "absent"), live))
+	d.prints(job, record(3))
+}
+
 func TestRotatedSetHasOneOrder(t *testing.T) {
 	records := []string{`{"n":1}`, `{"n":2}`, `{"n":3}`}
 	for _, names := range [][]string{
