@@ -638,3 +638,26 @@ func TestUnreadFileIsFoundInOldDir(t *testing.T) {
 		require.ElementsMatch(t, []string{"b", "c"}, strings.Fields(c.quiet()))
 	})
 }
+
+// Two workers have files that begin alike, and a run has stopped before the second one. Both rotate, and all files are
+// then copied without their times. The unread place must not take the first worker's file, which was read in part.
+func TestUnreadFileIsNotFoundAmongThoseOfOtherWorker(t *testing.T) {
+	padding := strings.Repeat("x", MaxHeadBytes)
+	for _, suffix := range []string{"-1.log", "-2.log", ".2.log", "2.log", "_002.log", ".log.1", "-2026-03-01.log", "-2026-03-01-1.log"} {
+		t.Run(suffix, func(t *testing.T) {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				c.deliver("worker1-app.log", padding+"a\n")
+				c.run()
+				c.deliver("worker2-app.log", padding+"b\n")
+				c.stops = true
+				c.run()
+
+				c.deliver("worker1-app"+suffix, padding+"a\n"+padding+"c\n")
+				c.deliver("worker1-app.log", "")
+				c.deliver("worker2-app"+suffix, padding+"b\n")
+				c.deliver("worker2-app.log", "")
+				require.ElementsMatch(t, []string{"b", "c"}, strings.Fields(strings.ReplaceAll(c.quiet(), padding, "")))
+			})
+		})
+	}
+}

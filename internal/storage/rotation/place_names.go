@@ -47,18 +47,31 @@ func (v *survey) differsByName(p *Place, s *Sibling) bool {
 		return false
 	}
 	oldNumbers, numbers := numbersIn(old), numbersIn(name)
-	if day != "" && len(numbers) > len(oldNumbers) { // Log4j adds a counter to the date.
+	addsNumber := len(numbers) > len(oldNumbers)
+	switch {
+	case addsNumber && day != "": // Log4j adds a counter to the date.
 		return false
+	case addsNumber && !extends(name, old): // No rotation makes worker1-5.log from worker2.log.
+		return true
 	}
 
 	// A rotation shifts a number to make room for another file. Most programs raise it. Log4j lowers it, but only in files
 	// that no longer grow.
 	madeRoom := (v.taken[oldDir+old] || v.taken[dir+old] || v.hasEmptyArchive(oldDir, old)) && !v.isLeftAsArchive(p)
-	raised := len(numbers) > len(oldNumbers) || len(numbers) == len(oldNumbers) && slices.CompareFunc(numbers, oldNumbers, CompareNames) > 0
+	raised := addsNumber || len(numbers) == len(oldNumbers) && slices.CompareFunc(numbers, oldNumbers, CompareNames) > 0
 	if raised {
 		return !madeRoom && !(p.IsRotated() && day == "")
 	}
 	return !madeRoom || len(numbers) < len(oldNumbers) || p.endsBefore(s)
+}
+
+// extends reports whether name is old with text inserted at one point.
+func extends(name, old string) bool {
+	n := 0
+	for n < min(len(name), len(old)) && name[n] == old[n] {
+		n++
+	}
+	return strings.HasSuffix(name[n:], old[n:])
 }
 
 // hasEmptyArchive reports whether dir has an empty archive of the file name that is not selected. A search of a directory
