@@ -22,6 +22,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -422,6 +423,11 @@ func TestAudit(t *testing.T) {
 	want, err := audit.Checkpoint(from)
 	require.NoError(t, err)
 	eventually(t, func() bool { got, _ := audit.Checkpoint(to); return bytes.Equal(want, got) })
+	// A following mirror marks the backup when it copies the groups, which may be after the last record.
+	eventually(t, func() bool {
+		ledger, err := mirrorfile.Read(offsets.In(store.Resolve(nil, to), ""))
+		return err == nil && ledger.Backup
+	})
 	_, err = wait(true)
 	require.ErrorIs(t, err, context.Canceled)
 	requireSigned(t, from, to, opts.SigningKey)
