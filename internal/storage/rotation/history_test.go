@@ -121,6 +121,7 @@ func TestRareHistories(t *testing.T) {
 		{"the archive of a quiet day expires", 1007, 528, shifted, 3},
 		{"the same in an old directory", 1010, 360, shifted, 3},
 		{"the first runs find no logs", 1007, 584, dated, 2},
+		{"two rotations shift a file past an expired archive", 214361479, 556, shiftedInfix, 3},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(c.seed, c.stream))

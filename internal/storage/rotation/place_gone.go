@@ -209,7 +209,8 @@ func (v *survey) wasShiftedOut(p *Place, logs *families) bool {
 		}
 		wasCurrent := q.RotatedFrom == p.RotatedFrom && filepath.Base(q.previous) == p.RotatedFrom
 		wasLower := CompareNames(q.previous, q.Path) < 0 && (q.Path == p.Path || hasLowerLastNumber(q.Path, p.Path))
-		return (wasCurrent || wasLower) && logs.of(q.previous) == logs.of(p.Path)
+		hasPassed := hasLowerLastNumber(q.previous, p.Path) && hasLowerLastNumber(p.Path, q.Path)
+		return (wasCurrent || wasLower || hasPassed) && logs.of(q.previous) == logs.of(p.Path)
 	})
 }
 

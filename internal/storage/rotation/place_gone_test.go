@@ -544,6 +544,25 @@ func TestShiftOfLowerNumbersShowsOldestFile(t *testing.T) {
 	})
 }
 
+// The second run takes app-0.log for the file that had only a header, so app-1.log seems to be the latest one. When that
+// has expired, only the shift of app-0.log past its number shows that it was older.
+func TestShiftPastNumberShowsOldestFile(t *testing.T) {
+	for rotations, warnings := range map[int]int{2: 0, 4: 1} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.deliver("app-0.log", "header\n")
+			require.Equal(t, "header", c.quiet())
+			for _, newest := range []int{3, 3 + rotations} {
+				for n := 2; n >= 0; n-- {
+					c.deliver(fmt.Sprintf("app-%d.log", n), "header\n"+linesFrom(newest-n, newest-n))
+				}
+				c.run()
+			}
+			require.Len(t, c.warnings, warnings, "after %d rotations", rotations)
+			require.Empty(t, c.failures)
+		})
+	}
+}
+
 // The names of these files sort after the shifted ones, but they are in use, and may have had unread records.
 func TestShiftDoesNotHideLossOfCurrentFile(t *testing.T) {
 	for _, current := range []string{"web1.log", "web2-0.log", "web2-5.log"} {
@@ -560,4 +579,20 @@ func TestShiftDoesNotHideLossOfCurrentFile(t *testing.T) {
 			require.Len(t, c.warnings, 1, current)
 		})
 	}
+}
+
+// The rotation of one worker's file raises no number that tells the workers apart.
+func TestRotationOfWorkerDoesNotHideLossOfAnother(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("worker-1.log", "a\n")
+		c.deliver("worker-2.log", "b\n")
+		c.put("worker-2.log", []byte("b\n"), time.Now().Add(time.Hour))
+		require.Equal(t, "a b", c.quiet())
+
+		c.move("worker-1.log", "worker-1.log.1")
+		c.deliver("worker-1.log", "c\n")
+		c.deliver("worker-2.log", "d\n")
+		c.run()
+		require.Len(t, c.warnings, 1)
+	})
 }
