@@ -64,6 +64,8 @@ func TestCleanCopyKeepsWholeRecords(t *testing.T) {
 		kinds := []lineDamage{lineDamages[r.IntN(len(lineDamages))], lineDamages[r.IntN(len(lineDamages))]}
 		var text, want string
 		var lost, afterLost, misleads bool
+		var lineIsTorn bool // the line that is being written has a part of a record
+		var enclosed bool   // some line has a whole record between two such parts
 		if r.IntN(8) == 0 {
 			text, want = indented(`[{"seq":-2},{"seq":-1}]`), `{"seq":-2}`+"\n"+`{"seq":-1}`+"\n"
 		}
@@ -78,8 +80,10 @@ func TestCleanCopyKeepsWholeRecords(t *testing.T) {
 			if kind := kinds[r.IntN(len(kinds))]; seq != long && r.IntN(4) == 0 && !(kind.ownLine && afterLost) {
 				damage = kind
 			}
-			afterLost = damage.lost
 			text += textIf(damage.ownLine && seq > 0 && !strings.HasSuffix(text, "\n"), "\n")
+			lineIsTorn = lineIsTorn && !strings.HasSuffix(text, "\n")
+			enclosed = enclosed || lineIsTorn && !afterLost && damage.lost
+			afterLost, lineIsTorn = damage.lost, lineIsTorn || damage.lost
 			text += damage.write(r, record)
 			want += textIf(!damage.lost, record+"\n")
 			lost, misleads = lost || damage.lost, misleads || damage.misleads
@@ -115,12 +119,24 @@ func TestCleanCopyKeepsWholeRecords(t *testing.T) {
 		if lost {
 			require.Contains(t, advice, "the copy drops", about)
 		}
-		// A record with a byte order mark that directly follows a torn "{" counts as part of the invalid text.
-		dropsInner := strings.Contains(text, "{"+jsonl.BOM) && strings.Contains(advice, "with any object inside it")
+		// An enclosed record counts as part of the invalid text. So does one with a byte order mark directly after a torn "{".
+		dropsInner := (enclosed || strings.Contains(text, "{"+jsonl.BOM)) && strings.Contains(advice, "with any object inside it")
 		if !misleads || !strings.Contains(advice, "check the copy there") && !dropsInner {
 			require.Equal(t, shorten(want), shorten(got), about)
 		}
 	}
+}
+
+// An object between two torn records on one line could be a value of the first, so the copy omits it and verify says so.
+func TestCleanCopyDropsObjectBetweenTornRecords(t *testing.T) {
+	const text = `{"seq":6}` + "\n" + `{"seq":7,"user":{"id":7{"seq":8,"user":{"id":7}}{"seq":9,"tags":["a","b"`
+	var advice, copied strings.Builder
+	require.Equal(t, exitInvalid, run([]string{"verify", "-"}, strings.NewReader(text), io.Discard, &advice))
+	require.Contains(t, advice.String(), "jlq cat --where true --on-bad skip > ")
+	require.Contains(t, advice.String(), "drops invalid text, with any object inside it, in 1 place, starting on line 2")
+
+	require.Zero(t, run(strings.Fields("cat --where true --on-bad skip -"), strings.NewReader(text), &copied, io.Discard))
+	require.Equal(t, `{"seq":6}`+"\n", copied.String())
 }
 
 // Reading by values would turn the objects and arrays inside such text into records.
